@@ -67,8 +67,10 @@ extension Kernel {
         hasOpenRestores = !staged.isEmpty
         for server in staged where !server.isObsolete {
             guard let staging = server.fleet.staging else { continue }
-            let timeout = FlotillaError(.timeout, "\(server.creation.id) \(stateOfRestore(server))")
-            engine.respond(.error(timeout), to: staging.waiters.removeExpired(at: now))
+            for (ticket, _) in staging.waiters.removeExpired(at: now) {
+                let timeout = FlotillaError(.timeout, "\(server.creation.id) \(stateOfRestore(server))")
+                engine.respond(.error(timeout), to: ticket)
+            }
             if !server.isWaitingForRestore, server.exposure == .activated {
                 finishRestoreIfLeader(server)
             } else if !server.isWaitingForRestore || staging.isAbandoned(at: now, isOpen: { engine.links[$0] != nil }) {

@@ -169,7 +169,8 @@ package struct SnapshotReceiver: Sendable {
     /// Returns the indexes of the log entries that the received snapshot needs. Call this method only after `finish`
     /// has succeeded.
     package func liveIndexes() async throws(StorageError) -> LiveIndexes {
-        guard case .verified = stage else { preconditionFailure("a snapshot that was not verified") }
+        guard case .verified(let file, _) = stage else { preconditionFailure("a snapshot that was not verified") }
+        guard file.liveCount > 0 else { return LiveIndexes() }
         var reader = try await SnapshotReader.open(name, in: directory, index: index, term: term, files: files)
         return try await reader.use { (reader) async throws(StorageError) in try await reader.liveIndexes() }
     }

@@ -145,9 +145,12 @@ extension ClusterConfiguration: WireCodable {
         let members = try reader.list(limit: Limits.members) { (reader) throws(WireError) -> Member in
             try Member(from: &reader)
         }
-        guard !members.isEmpty, Set(members.map(\.uid)).count == members.count,
-            Set(members.map(\.id)).count == members.count
-        else { throw WireError(.malformed, "a configuration without members or with the same one twice") }
+        let hasDuplicate = members.indices.contains { last in
+            members[..<last].contains { $0.uid == members[last].uid || $0.id == members[last].id }
+        }
+        guard !members.isEmpty, !hasDuplicate else {
+            throw WireError(.malformed, "a configuration without members or with the same one twice")
+        }
         self.init(members: members)
     }
 }

@@ -145,6 +145,21 @@ extension FlotillaClient {
         guard case .done = response else { throw response.unexpected }
     }
 
+    /// Returns the members of a cluster according to `leader`, without looking for the cluster by its name.
+    package func members(ledBy leader: ServerPlace, timeout: Duration) async throws -> MemberList {
+        let response = try await send(.members(leader.uid), to: leader.address, of: leader.id.node, deadline(timeout))
+        guard case .memberList(let list) = response else { throw response.unexpected }
+        return list
+    }
+
+    /// Waits until a member has applied the entry at `index`.
+    package func waitUntilApplied(_ index: LogIndex, by server: ServerPlace, timeout: Duration) async throws {
+        let request = ClientRequest.awaitApplied(
+            server.uid, AppliedEntry(index: index), timeoutMilliseconds: deadline(timeout).millisecondsLeft)
+        let response = try await send(request, to: server.address, of: server.id.node, deadline(timeout * 2))
+        guard case .done = response else { throw response.unexpected }
+    }
+
     /// Returns the status of a staged member, or `nil` if its node has no such member.
     package func status(ofStaged server: ServerPlace, timeout: Duration) async throws -> NodeOverview.Server? {
         try await firstPageOfOverview(at: server.address, timeout: timeout).restores.first { $0.uid == server.uid }

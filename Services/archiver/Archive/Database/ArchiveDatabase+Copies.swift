@@ -22,26 +22,26 @@ extension ArchiveDatabase {
     func copyStates() throws -> [CopyState] {
         try reader.read { db in
             try CopyState.fetchAll(
-                db,
-                sql: """
-                    WITH state AS (
-                      SELECT clusterID, max(id) AS newest, copied.snapshot AS copied,
-                        min(CASE WHEN id > coalesce(copied.snapshot, 0) THEN archivedAt END) AS uncopiedAt
-                      FROM snapshot LEFT JOIN copied USING (clusterID) GROUP BY clusterID
-                    ), base AS (
-                      SELECT state.*, term, fileBytes + entryBytes AS bytes,
-                        max(snapshot.logIndex, coalesce(copiedLog.logIndex, 0)) AS through
-                      FROM state JOIN snapshot ON id = newest LEFT JOIN copiedLog ON copiedLog.clusterID = state.clusterID
-                    )
-                    SELECT clusterID, newest, copied, uncopiedAt, isCopied AS isDeletionCopied, CASE WHEN bytes > ? THEN (
-                      SELECT archivedAt FROM logChunk
-                      WHERE clusterID = base.clusterID AND lastIndex > through AND lastTerm >= term
-                        AND firstIndex >= coalesce((
-                          SELECT max(firstIndex) FROM logChunk WHERE clusterID = base.clusterID AND firstIndex <= through
-                        ), 0)
-                      ORDER BY firstIndex LIMIT 1) END AS uncopiedLogAt
-                    FROM base LEFT JOIN deleted USING (clusterID) ORDER BY newest
-                    """, arguments: [SnapshotDeferral.smallBytes])
+                db.cachedStatement(
+                    sql: """
+                        WITH state AS (
+                          SELECT clusterID, max(id) AS newest, copied.snapshot AS copied,
+                            min(CASE WHEN id > coalesce(copied.snapshot, 0) THEN archivedAt END) AS uncopiedAt
+                          FROM snapshot LEFT JOIN copied USING (clusterID) GROUP BY clusterID
+                        ), base AS (
+                          SELECT state.*, term, fileBytes + entryBytes AS bytes,
+                            max(snapshot.logIndex, coalesce(copiedLog.logIndex, 0)) AS through
+                          FROM state JOIN snapshot ON id = newest LEFT JOIN copiedLog ON copiedLog.clusterID = state.clusterID
+                        )
+                        SELECT clusterID, newest, copied, uncopiedAt, isCopied AS isDeletionCopied, CASE WHEN bytes > ? THEN (
+                          SELECT archivedAt FROM logChunk
+                          WHERE clusterID = base.clusterID AND lastIndex > through AND lastTerm >= term
+                            AND firstIndex >= coalesce((
+                              SELECT max(firstIndex) FROM logChunk WHERE clusterID = base.clusterID AND firstIndex <= through
+                            ), 0)
+                          ORDER BY firstIndex LIMIT 1) END AS uncopiedLogAt
+                        FROM base LEFT JOIN deleted USING (clusterID) ORDER BY newest
+                        """), arguments: [SnapshotDeferral.smallBytes])
         }
     }
 
@@ -53,14 +53,15 @@ extension ArchiveDatabase {
     func nextCopy(of cluster: String, isOfLog: Bool) throws -> ArchiveCopy {
         let (snapshot, hasDuplicateName, copiedIndex) = try reader.read { db in
             let sql = "SELECT * FROM snapshot WHERE id = (SELECT max(id) FROM snapshot WHERE clusterID = ?)"
-            guard let snapshot = try ArchivedSnapshot.fetchOne(db, sql: sql, arguments: [cluster]) else {
+            guard let snapshot = try ArchivedSnapshot.fetchOne(db.cachedStatement(sql: sql), arguments: [cluster])
+            else {
                 throw ArchiveError(.notFound, "the archive has no snapshot of the cluster \(cluster)")
             }
             let duplicate = try Int.fetchOne(
-                db, sql: "SELECT 1 FROM snapshot WHERE cluster = ? AND clusterID <> ? LIMIT 1",
+                db.cachedStatement(sql: "SELECT 1 FROM snapshot WHERE cluster = ? AND clusterID <> ? LIMIT 1"),
                 arguments: [snapshot.cluster, cluster])
             let copied = try Int64.fetchOne(
-                db, sql: "SELECT logIndex FROM copiedLog WHERE clusterID = ?", arguments: [cluster])
+                db.cachedStatement(sql: "SELECT logIndex FROM copiedLog WHERE clusterID = ?"), arguments: [cluster])
             return (snapshot, duplicate != nil, copied ?? 0)
         }
         if let time = try recordedDeletion(of: cluster) {
@@ -104,7 +105,8 @@ extension ArchiveDatabase {
         try writeAlone(adding: 0) { db in
             for log in logs {
                 let row = try source.reader.read {
-                    try Row.fetchOne($0, sql: "SELECT \(columns) FROM logChunk WHERE id = ?", arguments: [log.id])
+                    try Row.fetchOne(
+                        $0.cachedStatement(sql: "SELECT \(columns) FROM logChunk WHERE id = ?"), arguments: [log.id])
                 }
                 guard let row else { throw ArchiveError(.notFound, "\(log.label) are not in the archive any more") }
                 try db.execute(

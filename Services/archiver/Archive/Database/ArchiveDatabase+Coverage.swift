@@ -98,7 +98,8 @@ extension ArchiveDatabase {
     func coverage(of cluster: String) throws -> Coverage? {
         try reader.read { db in
             guard try db.tableExists("coverage") else { return nil }
-            return try Coverage.fetchOne(db, sql: "SELECT * FROM coverage WHERE clusterID = ?", arguments: [cluster])
+            return try Coverage.fetchOne(
+                db.cachedStatement(sql: "SELECT * FROM coverage WHERE clusterID = ?"), arguments: [cluster])
         }
     }
 }

@@ -70,7 +70,8 @@ extension ArchiveDatabase {
     func recordedDeletion(of cluster: String) throws -> Int64? {
         try reader.read { db in
             guard try db.tableExists("deleted") else { return nil }
-            return try Int64.fetchOne(db, sql: "SELECT time FROM deleted WHERE clusterID = ?", arguments: [cluster])
+            return try Int64.fetchOne(
+                db.cachedStatement(sql: "SELECT time FROM deleted WHERE clusterID = ?"), arguments: [cluster])
         }
     }
 }

@@ -52,11 +52,11 @@ extension ArchiveDatabase {
     func logs(of cluster: String, after snapshot: ArchivedSnapshot? = nil) throws -> [ArchivedLog] {
         try reader.read { db in
             try ArchivedLog.fetchAll(
-                db,
-                sql: """
-                    SELECT \(Self.columns) FROM logChunk WHERE clusterID = ? AND lastIndex > ? AND lastTerm >= ?
-                    ORDER BY firstIndex
-                    """, arguments: [cluster, snapshot?.logIndex ?? .min, snapshot?.term ?? .min])
+                db.cachedStatement(
+                    sql: """
+                        SELECT \(Self.columns) FROM logChunk WHERE clusterID = ? AND lastIndex > ? AND lastTerm >= ?
+                        ORDER BY firstIndex
+                        """), arguments: [cluster, snapshot?.logIndex ?? .min, snapshot?.term ?? .min])
         }
     }
 
@@ -92,7 +92,7 @@ extension ArchiveDatabase {
     func firstSnapshot(of cluster: ClusterID, from index: LogIndex) throws -> LogIndex? {
         try reader.read { db in
             try Int64.fetchOne(
-                db, sql: "SELECT min(logIndex) FROM snapshot WHERE clusterID = ? AND logIndex >= ?",
+                db.cachedStatement(sql: "SELECT min(logIndex) FROM snapshot WHERE clusterID = ? AND logIndex >= ?"),
                 arguments: [cluster.description, Int64(clamping: index.rawValue)]
             ).map { LogIndex(UInt64(clamping: $0)) }
         }
@@ -103,13 +103,13 @@ extension ArchiveDatabase {
     func next(after last: LastReachableEntry, of cluster: String) throws -> (index: Int64, time: Int64)? {
         try reader.read { db in
             let row = try Row.fetchOne(
-                db,
-                sql: """
-                    SELECT firstIndex AS entry, firstTime AS time FROM logChunk
-                    WHERE clusterID = ?1 AND firstIndex > ?2 AND lastTerm >= ?3
-                    UNION ALL SELECT logIndex, time FROM snapshot WHERE clusterID = ?1 AND logIndex > ?2 AND term >= ?3
-                    ORDER BY entry LIMIT 1
-                    """, arguments: [cluster, last.index, last.term])
+                db.cachedStatement(
+                    sql: """
+                        SELECT firstIndex AS entry, firstTime AS time FROM logChunk
+                        WHERE clusterID = ?1 AND firstIndex > ?2 AND lastTerm >= ?3
+                        UNION ALL SELECT logIndex, time FROM snapshot WHERE clusterID = ?1 AND logIndex > ?2 AND term >= ?3
+                        ORDER BY entry LIMIT 1
+                        """), arguments: [cluster, last.index, last.term])
             guard let row, let entry = Int64.fromDatabaseValue(row["entry"]),
                 let time = Int64.fromDatabaseValue(row["time"])
             else { return nil }
@@ -121,7 +121,8 @@ extension ArchiveDatabase {
     func lastLog(of cluster: String) throws -> ArchivedLog? {
         try reader.read { db in
             try ArchivedLog.fetchOne(
-                db, sql: "SELECT \(Self.columns) FROM logChunk WHERE clusterID = ? ORDER BY firstIndex DESC LIMIT 1",
+                db.cachedStatement(
+                    sql: "SELECT \(Self.columns) FROM logChunk WHERE clusterID = ? ORDER BY firstIndex DESC LIMIT 1"),
                 arguments: [cluster])
         }
     }
@@ -159,7 +160,8 @@ extension ArchiveDatabase {
     func entries(of log: ArchivedLog) throws -> ByteBuffer {
         let chunk = try reader.read { db -> Chunk in
             let row = try Row.fetchOne(
-                db, sql: "SELECT rawBytes, checksum, data FROM logChunk WHERE id = ?", arguments: [log.id])
+                db.cachedStatement(sql: "SELECT rawBytes, checksum, data FROM logChunk WHERE id = ?"),
+                arguments: [log.id])
             guard let row else { throw ArchiveError(.notFound, "\(log.label) are not in the archive any more") }
             guard let rawBytes = Int.fromDatabaseValue(row["rawBytes"]),
                 let number = Int64.fromDatabaseValue(row["checksum"]), let checksum = UInt32(exactly: number),

@@ -31,7 +31,8 @@ extension ArchiveDatabase {
     func prune(_ retention: Retention, ofIdentity cluster: String) throws -> Removed {
         let snapshots = try removeSnapshots(retention.superfluous(among: candidates(of: cluster)))
         let oldest = try reader.read { db in
-            try Int64.fetchOne(db, sql: "SELECT min(logIndex) FROM snapshot WHERE clusterID = ?", arguments: [cluster])
+            try Int64.fetchOne(
+                db.cachedStatement(sql: "SELECT min(logIndex) FROM snapshot WHERE clusterID = ?"), arguments: [cluster])
         }
         let logs = try removeLogs(of: cluster, through: oldest ?? 0)
         if snapshots + logs > 0 { try shrink() }
@@ -45,9 +46,10 @@ extension ArchiveDatabase {
             let gone = Set(retention.superfluous(among: snapshots))
             let logs = try reader.read { db in
                 try Int.fetchOne(
-                    db,
-                    sql:
-                        "SELECT count(*) FROM logChunk WHERE clusterID = ? AND lastIndex <= (SELECT logIndex FROM snapshot WHERE id = ?)",
+                    db.cachedStatement(
+                        sql:
+                            "SELECT count(*) FROM logChunk WHERE clusterID = ? AND lastIndex <= (SELECT logIndex FROM snapshot WHERE id = ?)"
+                    ),
                     arguments: [cluster, snapshots.first { !gone.contains($0.id) }?.id])
             }
             return (sum.snapshots + gone.count, sum.logs + (logs ?? 0))
@@ -116,7 +118,9 @@ extension ArchiveDatabase {
     private func removeLogs(of cluster: String, through index: Int64) throws -> Int {
         let old = "SELECT id FROM logChunk WHERE clusterID = ?1 AND firstIndex <= ?2 AND lastIndex <= ?2"
         var count = 0
-        while try pool.read({ try Int64.fetchOne($0, sql: "\(old) LIMIT 1", arguments: [cluster, index]) }) != nil {
+        while try pool.read({
+            try Int64.fetchOne($0.cachedStatement(sql: "\(old) LIMIT 1"), arguments: [cluster, index])
+        }) != nil {
             count += try removing { db in
                 try db.execute(
                     sql: "DELETE FROM logChunk WHERE id IN (\(old) ORDER BY firstIndex LIMIT \(Self.logsAtOnce))",
@@ -138,7 +142,7 @@ extension ArchiveDatabase {
             FROM snapshot WHERE clusterID = ?1 ORDER BY term, logIndex
             """
         return try reader.read { db in
-            try Row.fetchAll(db, sql: sql, arguments: [cluster]).map { row in
+            try Row.fetchAll(db.cachedStatement(sql: sql), arguments: [cluster]).map { row in
                 guard let id = Int64.fromDatabaseValue(row["id"]),
                     let archivedAt = Int64.fromDatabaseValue(row["archivedAt"]),
                     let beginsLog = Bool.fromDatabaseValue(row["beginsLog"])

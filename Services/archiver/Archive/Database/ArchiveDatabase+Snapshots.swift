@@ -8,11 +8,11 @@ extension ArchiveDatabase {
     package func snapshots(of cluster: String? = nil) throws -> [ArchivedSnapshot] {
         try reader.read { db in
             try ArchivedSnapshot.fetchAll(
-                db,
-                sql: """
-                    SELECT * FROM snapshot WHERE ?1 IS NULL OR cluster = ?1
-                    ORDER BY cluster, clusterID, logIndex, term
-                    """, arguments: [cluster])
+                db.cachedStatement(
+                    sql: """
+                        SELECT * FROM snapshot WHERE ?1 IS NULL OR cluster = ?1
+                        ORDER BY cluster, clusterID, logIndex, term
+                        """), arguments: [cluster])
         }
     }
 
@@ -68,7 +68,8 @@ extension ArchiveDatabase {
     func chunk(_ position: Int, of snapshot: ArchivedSnapshot) throws -> Chunk? {
         try reader.read { db in
             let row = try Row.fetchOne(
-                db, sql: "SELECT kind, rawBytes, checksum, data FROM snapshotChunk WHERE snapshot = ? AND number = ?",
+                db.cachedStatement(
+                    sql: "SELECT kind, rawBytes, checksum, data FROM snapshotChunk WHERE snapshot = ? AND number = ?"),
                 arguments: [snapshot.id, position])
             guard let row else { return nil }
             guard let kind = (String.fromDatabaseValue(row["kind"])).flatMap(ChunkKind.init),

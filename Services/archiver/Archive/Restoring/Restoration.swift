@@ -182,7 +182,8 @@ struct Restoration {
         }
         guard !isFrozen else { return Outcome(end: end, voters: [node]) }
         let restored = RestoredMembers(
-            client: client, name: name, cluster: member.cluster, replaced: setting.replacement?.cluster, step: step,
+            client: client, name: name, cluster: member.cluster, replaced: setting.replacement?.cluster,
+            firstLeader: (member.place, log.last.index), step: step,
             report: report)
         let size = setting.placement.isManaged && setting.site.storesIntent ? setting.placement.size : nil
         return Outcome(end: end, voters: try await restored.complete(on: setting.placement.nodes, managedSize: size))

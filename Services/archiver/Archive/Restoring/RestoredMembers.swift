@@ -14,6 +14,9 @@ struct RestoredMembers {
     let cluster: ClusterID
     /// The deleted cluster that had the name before.
     var replaced: ClusterID?
+    /// The member that has just become the cluster's first leader, and its last restored entry. Asking this member needs
+    /// no search for the cluster.
+    var firstLeader: (place: ServerPlace, restored: LogIndex)?
     /// Callbacks for progress messages: `step` announces each step, and `report` explains a long wait.
     let step: (String) -> Void
     let report: (String) -> Void
@@ -24,17 +27,20 @@ struct RestoredMembers {
     /// - Returns: The nodes of the voters. They differ from `nodes` if an operator or healing has moved a member.
     /// - Throws: `RestoreFailure`.
     func complete(on nodes: [NodeName], managedSize: Int? = nil) async throws -> [NodeName] {
-        var voters: [NodeName] = []
+        var (voters, leader) = ([NodeName](), firstLeader?.place)
         var (progressAt, reportedAt, pause) = (ContinuousClock.now, ContinuousClock.now, Duration.milliseconds(25))
         if nodes.count > 1 { step("waiting for the members on \(nodes.map(\.description).joined(separator: ", "))") }
+        if let (place, restored) = firstLeader {
+            // The leader appends its configuration, a no-op, and a promotion for each other member. Waiting for those
+            // entries only saves polls, so an error does not matter.
+            try? await client.waitUntilApplied(restored + 1 + nodes.count, by: place, timeout: .seconds(2))
+        }
         do {
             while true {
-                let members = try await retrying.run("the members of \(name)") {
-                    try await client.anyCluster(name).members(timeout: Self.timeout).configuration
-                }
+                let members = try await currentMembers(asking: &leader)
                 let present = members.voters.filter { $0.uid != members.move?.new }.map(\.id.node)
                 if present.count >= nodes.count {
-                    try await checkIdentity()
+                    if leader == nil { try await checkIdentity() }
                     if let managedSize, !members.isManaged {
                         try await retrying.run("the size of \(name) to be stored") {
                             try await client.anyCluster(name).resize(to: managedSize, timeout: Self.timeout)
@@ -69,6 +75,19 @@ struct RestoredMembers {
     }
 
     private var retrying: Retrying { Retrying(timeout: Self.copyTime, report: report) }
+
+    /// Returns the members according to `leader`. If that member does not respond as the leader, sets `leader` to `nil`,
+    /// and asks the leader of whichever cluster has the name.
+    private func currentMembers(asking leader: inout ServerPlace?) async throws -> ClusterConfiguration {
+        // The error needs no report, because the search by name follows.
+        if let leader, let list = try? await client.members(ledBy: leader, timeout: .seconds(1)) {
+            return list.configuration
+        }
+        leader = nil
+        return try await retrying.run("the members of \(name)") {
+            try await client.anyCluster(name).members(timeout: Self.timeout).configuration
+        }
+    }
 
     /// Throws if the name now belongs to a later cluster.
     private func checkIdentity() async throws {

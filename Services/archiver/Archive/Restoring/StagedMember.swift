@@ -28,7 +28,7 @@ struct StagedMember {
 
     /// Waits only a minute for an unreachable node, because a repeated restore can use another node.
     private var retrying: Retrying { Retrying(outageTimeout: Self.timeout, report: report) }
-    private var place: ServerPlace { ServerPlace(id: member.id, uid: member.uid, address: node.address) }
+    var place: ServerPlace { ServerPlace(id: member.id, uid: member.uid, address: node.address) }
 
     init(
         client: FlotillaClient, source: any RestoreSource, verified: VerifiedSource, name: ClusterName,
