@@ -4,11 +4,12 @@ import FlotillaWire
 ///
 /// A configuration takes effect as soon as it is appended. If its entry is truncated, the previous configuration takes
 /// effect again (Ongaro and Ousterhout 2014, section 6).
+@usableFromInline
 struct ConfigurationHistory: Sendable {
-    typealias Item = (index: LogIndex, configuration: ClusterConfiguration)
+    @usableFromInline typealias Item = (index: LogIndex, configuration: ClusterConfiguration)
 
     /// The configurations in ascending order of log index. Never empty.
-    private(set) var items: [Item] { didSet { isSingle = items.count == 1 } }
+    @usableFromInline private(set) var items: [Item] { didSet { isSingle = items.count == 1 } }
     /// Whether `items` has exactly one element. Cached so that the check on every commit does not load the array from
     /// memory.
     private var isSingle = false
@@ -26,7 +27,7 @@ struct ConfigurationHistory: Sendable {
     }
 
     /// The configuration in effect, with the index of its log entry.
-    var latest: Item { items[items.count - 1] }
+    @inlinable var latest: Item { items[items.count - 1] }
 
     /// The configuration before the latest, or the latest configuration if there is no other.
     var previous: ClusterConfiguration { items[max(0, items.count - 2)].configuration }

@@ -75,7 +75,7 @@ extension RaftServer {
 
     /// Whether this member is the leader although it is not a voter in the latest configuration. It steps down once
     /// that configuration is committed.
-    package var isRetiring: Bool { role == .leader && !isVoter }
+    @inlinable package var isRetiring: Bool { role == .leader && !isVoter }
 
     /// Makes a leader that has been removed or demoted step down, once that change is committed and the followers have
     /// been sent the commit index. The voter with the highest match index is asked to take over (Ongaro 2014, section

@@ -21,9 +21,9 @@ extension RaftServer {
     /// and passes that value back in `Event.entriesDurable`.
     @inlinable package var logEpoch: LogEpoch { durableLog.epoch }
     /// The configuration in effect, which is the latest configuration in the log, whether or not it is committed.
-    package var configuration: ClusterConfiguration { configurations.latest.configuration }
+    @inlinable package var configuration: ClusterConfiguration { configurations.latest.configuration }
     /// The log index of the configuration in effect.
-    package var configurationIndex: LogIndex { configurations.latest.index }
+    @inlinable package var configurationIndex: LogIndex { configurations.latest.index }
     /// The index of the latest committed configuration.
     package var committedConfigurationIndex: LogIndex { configurations.committed(at: commitIndex).index }
     /// The latest committed configuration.
@@ -97,7 +97,7 @@ extension RaftServer: CustomStringConvertible {
 
 extension RaftServer {
     /// Whether the connection to the node of the member `uid` is up.
-    package func isUp(_ uid: ServerUID) -> Bool { upServers.contains(uid) }
+    @inlinable package func isUp(_ uid: ServerUID) -> Bool { upServers.contains(uid) }
 
     // The following methods run for every message or command. They change nothing, and are `mutating` only because the
     // compiler would otherwise copy the whole `RaftServer` for a call from another module.

@@ -77,10 +77,10 @@ package struct RaftServer: Sendable {
     @usableFromInline var durableLog: DurableLog
     /// The flow-control limits and the reply timeout for replication, copied from `settings`.
     let window: Window
-    var configurations: ConfigurationHistory
+    @usableFromInline var configurations: ConfigurationHistory
     /// All other members, in the order of the latest configuration.
     var peers: [Peer] = []
-    var isVoter = false
+    @usableFromInline var isVoter = false
     var quorum = Quorum()
     /// The format level of the latest configuration.
     package internal(set) var formatLevel = FormatLevel.original
@@ -140,7 +140,7 @@ package struct RaftServer: Sendable {
     package let settings: RaftSettings
     /// The IDs of the replicas whose nodes are connected. Includes replicas outside the configuration, because they may
     /// be added later.
-    var upServers: [ServerUID] = []
+    @usableFromInline var upServers: [ServerUID] = []
     /// Whether this member has ever appeared in a configuration in its own log. `false` while the member is still
     /// joining.
     package internal(set) var hasBeenMember = false

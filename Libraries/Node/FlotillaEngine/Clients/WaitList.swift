@@ -2,11 +2,12 @@ import FlotillaConsensus
 import FlotillaWire
 
 /// Identifies a client request, so that the node can respond to the request later.
+@usableFromInline
 package struct RequestTicket {
     package let link: LinkID
     package let correlation: UInt64
     /// The time at which the request times out if it has no response yet.
-    package let deadline: Instant
+    @usableFromInline package let deadline: Instant
 
     package init(link: LinkID, correlation: UInt64, deadline: Instant) {
         (self.link, self.correlation, self.deadline) = (link, correlation, deadline)
@@ -15,17 +16,22 @@ package struct RequestTicket {
 
 /// A list of pending requests, each stored with the value that it is waiting for. The caller that removes a request
 /// from the list must respond to the request.
+///
+/// Most lists are empty, and are checked often. The check for an empty list is therefore inlinable, so that it needs no
+/// type metadata.
+@usableFromInline
 package struct WaitList<Awaited> {
-    package typealias Waiter = (ticket: RequestTicket, awaited: Awaited)
+    @usableFromInline package typealias Waiter = (ticket: RequestTicket, awaited: Awaited)
 
-    private var waiters: [Waiter] = []
+    @usableFromInline var waiters: [Waiter] = []
 
     package init() {}
 
-    package var isEmpty: Bool { waiters.isEmpty }
+    @inlinable package var isEmpty: Bool { waiters.isEmpty }
     package var count: Int { waiters.count }
     package var isFull: Bool { waiters.count >= Limits.openCommandsPerConnection }
 
+    @inlinable
     package func contains(where condition: (Awaited) -> Bool) -> Bool { waiters.contains { condition($0.awaited) } }
 
     package mutating func add(_ ticket: RequestTicket, for awaited: Awaited) { waiters.append((ticket, awaited)) }
@@ -43,6 +49,7 @@ package struct WaitList<Awaited> {
     }
 
     /// Removes and returns the requests that satisfy `condition`, in list order.
+    @usableFromInline
     package mutating func remove(where condition: (Waiter) -> Bool) -> [Waiter] {
         let taken = waiters.filter(condition)
         if !taken.isEmpty { waiters.removeAll(where: condition) }
@@ -57,7 +64,10 @@ package struct WaitList<Awaited> {
         return taken
     }
 
-    package mutating func removeExpired(at now: Instant) -> [Waiter] { remove { $0.ticket.deadline <= now } }
+    @inlinable
+    package mutating func removeExpired(at now: Instant) -> [Waiter] {
+        isEmpty ? [] : remove { $0.ticket.deadline <= now }
+    }
 
-    package mutating func drain() -> [Waiter] { remove { _ in true } }
+    @inlinable package mutating func drain() -> [Waiter] { exchange(&waiters, with: []) }
 }

@@ -13,13 +13,13 @@ extension Engine {
     /// A higher version prevents a rollback to the earlier code, so the leader must first have applied the existing log
     /// successfully.
     func raiseVersion(of server: HostedServer) {
+        // Skip the check unless its inputs have changed, because it runs every second for thousands of clusters and its
+        // result rarely changes.
+        guard server.versionNewsSeen != versionNews || server.isVersionUndecided else { return }
         guard server.core.role == .leader, server.core.readyToServe, server.core.transferTarget == nil,
             server.core.endIndex == nil, !server.core.isRetiring, server.applied >= server.versionProposedAt,
             server.failure == nil, server.appliedTerm == server.core.term
         else { return }
-        // Skip the check unless its inputs have changed, because it runs every second for thousands of clusters and its
-        // result rarely changes.
-        guard server.versionNewsSeen != versionNews || server.isVersionUndecided else { return }
         server.isVersionUndecided = false
         let version = delegate.versionToRun(server)
         guard version > server.machineVersion else {

@@ -86,7 +86,7 @@ extension HostedServer {
             || !lowPriority.isEmpty
             || log.isTransferring || core.role == .leader && cannotServe || !comparison.open.isEmpty
             || distrust?.needsChecks == true || nextReplacementRequest != nil || hasOpenMove && core.role == .leader
-            || core.isAtGate || heldBack != nil
+            || core.isGated && core.isAtGate || heldBack != nil
     }
 
     /// Whether the once-per-second sweep must visit the member even when the member is idle.

@@ -58,7 +58,7 @@ extension Kernel {
 
     private func checkMembers() {
         for server in engine.trackedServers where !server.isObsolete {
-            if server.core.isAtGate { checkGate(of: server) }
+            if server.core.isGated, server.core.isAtGate { checkGate(of: server) }
             if server.hasOpenMove { continueMove(of: server) }
             engine.repeatRequestsToLeader(of: server)
         }

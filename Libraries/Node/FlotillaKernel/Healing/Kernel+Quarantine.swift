@@ -81,8 +81,9 @@ extension Kernel {
     /// Forgets the unusable members whose removal is committed, and asks their nodes to start the replacements. A node
     /// must not be asked earlier, because it deletes the old member.
     func forgetReplacedMembers(of server: HostedServer) {
+        guard !server.fleet.unusable.isEmpty else { return }
         let (latest, committed) = (server.core.configuration, server.core.committedConfiguration)
-        guard !server.fleet.unusable.isEmpty,
+        guard
             server.fleet.unusable.update(at: now, hasLeft: { latest.member($0) == nil && committed.member($0) == nil }),
             server.core.role == .leader
         else { return }

@@ -116,6 +116,7 @@ extension Kernel {
         if member.appliesEntries, server.core.leader != nil, readiness.beginRead(on: uid) {
             // `unowned` is safe because only this kernel's engine calls the closure.
             engine.lookConsistently(at: server) { [unowned self] in
+                // The error needs no report, because a failed read is repeated.
                 readiness.endRead(on: uid, succeeded: (try? $0.get()) != nil)
             }
         }

@@ -65,7 +65,7 @@ extension Kernel {
     /// adopted. Called once a second.
     func raiseFormatLevel(of server: HostedServer) {
         let format = FormatRules(server.core.configuration.formatLevel)
-        guard server.core.membershipRefusal == nil, format.isUpgradable else { return }
+        guard format.isUpgradable, server.core.membershipRefusal == nil else { return }
         let level = FormatRules.commonLevel(of: server.core.configuration.members, in: roster)
         guard format.needsUpgrade(to: level) else { return }
         let history =
