@@ -33,6 +33,8 @@ package struct Scenario: Equatable, Sendable {
         case rivals = "members go on alone without knowing of each other, and one history is kept"
         case handovers = "a machine has effects while its leader hands over"
         case coveredRepair = "a segment is damaged of which a snapshot covers the beginning"
+        case lostChange = "a partitioned leader changes the members"
+        case unreadableTail = "a leader can't read an uncommitted entry that no other member has"
         case keptData = "a cluster is deleted, and what its nodes keep of it is read"
         case lostValue = "a value is damaged on all members, and then written again"
         case badSector = "a value lies in a sector that one member can't read"
@@ -179,10 +181,12 @@ package struct Scenario: Equatable, Sendable {
         let forRestores = draw(from: [.replacement], perMille: 150, &random)
         random = Randomness.of("trial of backlogs", seed: seed)
         let forBacklogs = draw(from: [.backlog], perMille: 100, &random)
+        random = Randomness.of("uncommitted entries", seed: seed)
+        let forUncommitted = draw(from: [.lostChange, .unreadableTail], perMille: 60, &random)
         return [
             forTrees, forChurn, forCarrying, forClients, forMembers, forHandovers, forRepairs, forDisks, forOperators,
             forLocks,
-            forTransfers, forRivals, forFeatures, forFleets, forRestores, forBacklogs,
+            forTransfers, forRivals, forFeatures, forFleets, forRestores, forBacklogs, forUncommitted,
         ].flatMap(\.self)
     }
 

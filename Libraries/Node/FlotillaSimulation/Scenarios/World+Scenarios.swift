@@ -60,6 +60,8 @@ extension World {
         case .rivals: tryRivals(nodes, scenarioClient, &random)
         case .handovers: tryHandovers(nodes, scenarioClient, &random)
         case .coveredRepair: tryCoveredRepair(nodes, scenarioClient, &random)
+        case .lostChange: tryLostChange(nodes, scenarioClient, &random)
+        case .unreadableTail: tryUnreadableTail(nodes, scenarioClient, &random)
         case .keptData: tryKeptData(nodes, scenarioClient, &random)
         case .lostValue: tryLostValue(nodes, scenarioClient, &random)
         case .badSector: tryBadSector(nodes, scenarioClient, &random)
