@@ -224,8 +224,12 @@ else ifeq ($(NAME),peers)
 	ops/need-packages $(PEERS)
 	FLOTILLA_TARGETS=$(FLEET),FlotillaEtcdCommand,QueueLoad $(RELEASE_BUILD)
 	Benchmarks/scripts/bench-peers $(FLAGS)
+else ifeq ($(NAME),features)
+	ops/need-packages etcd-server jq
+	FLOTILLA_TARGETS=$(FLEET),FlotillaEtcdCommand,FlotillaSQSCommand,CallLoad $(RELEASE_BUILD)
+	Benchmarks/scripts/bench-features $(FLAGS)
 else
-	$(if $(filter $(NAME),$(BENCHMARKS)),,$(error There is no benchmark '$(NAME)'. Choose one of: peers $(BENCHMARKS)))
+	$(if $(filter $(NAME),$(BENCHMARKS)),,$(error There is no benchmark '$(NAME)'. Choose one of: features peers $(BENCHMARKS)))
 	FLOTILLA_TARGETS=$(NAME) $(BENCHMARK_BUILD)
 	ulimit -Sn hard && .build/pieces/release/$(NAME) $(FLAGS)
 endif

@@ -439,6 +439,8 @@ let testTargets: [Target] = [
     // A producer and a worker of a queue, for `make bench`.
     program(
         "QueueLoad", in: "Benchmarks/Sources/QueueLoad", inlinedModules + ["Flotilla", "FlotillaMachines", nioCore]),
+    // Each call of the built-in state machines, for `make bench NAME=features`.
+    program("CallLoad", in: "Benchmarks/Sources/CallLoad", inlinedModules + ["Flotilla", "FlotillaMachines", nioCore]),
     // A client of the SQS gateway, for `make bench`.
     program("SQSLoad", in: "Benchmarks/Sources/SQSLoad", ["FlotillaText", crypto, nioCore, nioPosix]),
     // An application with an embedded node, for the soak test.
