@@ -25,7 +25,8 @@ def archive(shell: Shell, count: int, *flags: str) -> Program:
     path = shell.fleet.folder / "archive.sqlite"
     program = shell.fleet.start(
         "archiver", BIN / ARCHIVER, "run", "--database", path, *shell.fleet.reach(), *flags)
-    until("the first backups", lambda: number(path, "SELECT count(DISTINCT clusterID) FROM snapshot") >= count, 600, 0.2)
+    query = "SELECT count(DISTINCT clusterID) FROM snapshot"
+    until("the first backups", lambda: number(path, query) >= count, 600, 0.2)
     return program
 
 

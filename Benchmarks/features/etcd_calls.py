@@ -18,7 +18,7 @@ def measure_calls(meter: Meter, client: Client, count: int, peer: str | None) ->
     def constant(name: str, path: str, /, **fields: Any) -> None:
         measure(name, lambda _: client.call(path, **fields))
 
-    def linear(name: str, path: str, times: int = 3, **fields: Any) -> None:
+    def linear(name: str, path: str, times: int = 3, /, **fields: Any) -> None:
         measure(name, lambda _: client.call(path, **fields), times, is_linear=True)
 
     def fill(start: str, keys: int, lease: int = 0) -> None:
@@ -60,7 +60,8 @@ def measure_calls(meter: Meter, client: Client, count: int, peer: str | None) ->
     measure("lock", lambda n: keys.append(client.call("lock/lock", name=b64(f"lock{n}"), lease=1)["key"]))
     measure("unlock", lambda n: client.call("lock/unlock", key=keys[n]))
     leaders: list[Any] = []
-    measure("campaign", lambda n: leaders.append(client.call("election/campaign", name=b64(f"e{n}"), lease=1)["leader"]))
+    measure("campaign",
+            lambda n: leaders.append(client.call("election/campaign", name=b64(f"e{n}"), lease=1)["leader"]))
     measure("proclaim", lambda n: client.call("election/proclaim", leader=leaders[n], value=b64("new")))
     constant("election leader", "election/leader", name=b64("e0"))
     measure("observe", lambda _: next(client.stream({"name": b64("e0")}, path="election/observe")))

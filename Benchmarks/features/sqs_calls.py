@@ -38,7 +38,8 @@ def calls(table: dict[str, Row], scale: int) -> None:
             call("CreateQueue", f"other{number}")
         call("CreateQueue", "dead")
         arn = call("GetQueueAttributes", "dead", AttributeNames=["QueueArn"])["Attributes"]["QueueArn"]
-        call("CreateQueue", Attributes={"RedrivePolicy": json.dumps({"deadLetterTargetArn": arn, "maxReceiveCount": 5})})
+        policy = json.dumps({"deadLetterTargetArn": arn, "maxReceiveCount": 5})
+        call("CreateQueue", Attributes={"RedrivePolicy": policy})
         batch = [{"Id": f"e{place}", "MessageBody": VALUE} for place in range(10)]
         for _ in range(900 * scale):
             call("SendMessageBatch", Entries=batch)
