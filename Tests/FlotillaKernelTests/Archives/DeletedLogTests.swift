@@ -1,4 +1,5 @@
 import FlotillaWire
+import NIOCore
 import Testing
 
 @testable import FlotillaEngine
