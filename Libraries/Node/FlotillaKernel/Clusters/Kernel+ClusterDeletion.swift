@@ -6,6 +6,8 @@ import NIOCore
 /// The state of a member that has applied and durably stored the `endOfLife` entry, which deletes its cluster.
 struct ClusterEnding {
     var since: Instant
+    /// Whether the member was the leader at that time. A leader steps down soon after its followers are deleted.
+    var wasLeader: Bool
     /// When the leader next sends the deletion to other nodes. `heardBy` contains the nodes that have acknowledged the
     /// deletion.
     var nextNotice: Instant
@@ -65,15 +67,22 @@ extension Kernel {
         guard server.applied >= end || needNotApply(server), server.core.durableIndex >= end else { return false }
         if server.fleet.ending == nil {
             guard !server.isLent || engine.isBlockedByJob(server) else { return false }
-            server.fleet.ending = ClusterEnding(since: now, nextNotice: now)
+            server.fleet.ending = ClusterEnding(since: now, wasLeader: server.core.role == .leader, nextNotice: now)
             engine.notifyEndOfLife(of: server)
             addToEnding(server)
         }
         var deleted = PeerMessage.DeletedCluster(cluster: server.creation.clusterID, index: end, term: term)
         deleted.history = server.core.configuration.history
         guard server.core.role != .leader || hasWaitedForOthers(server, deleted) else { return false }
+        guard !waitsForArchivers(server, before: end) else { return false }
         deleteWithCluster(server, deleted)
         return true
+    }
+
+    /// Returns whether `server` is the last member of a deleted cluster, and has writes that an archiver has not read.
+    private func waitsForArchivers(_ server: HostedServer, before end: LogIndex) -> Bool {
+        guard let ending = server.fleet.ending, ending.wasLeader else { return false }
+        return now < ending.since + Self.deletionTimeout && engine.isLogUnread(before: end, of: server)
     }
 
     /// Returns whether `server` may be deleted without applying the `endOfLife` entry, because its state machine has
@@ -92,8 +101,7 @@ extension Kernel {
     /// Sends the cluster's deletion to all nodes that do not receive it through log replication. Any such node may host
     /// a stopped or removed member, which would block a new cluster with the same name on that node.
     ///
-    /// - Returns: whether all running nodes have acknowledged the deletion and all archivers have read the log, or
-    ///   `deletionTimeout` has elapsed.
+    /// - Returns: whether all running nodes have acknowledged the deletion, or `deletionTimeout` has elapsed.
     private func hasWaitedForOthers(_ server: HostedServer, _ end: PeerMessage.DeletedCluster) -> Bool {
         guard let ending = server.fleet.ending, now < ending.since + Self.deletionTimeout else { return true }
         let following = server.members.filter { server.core.isUp($0.uid) }
@@ -105,7 +113,7 @@ extension Kernel {
             server.fleet.ending?.nextNotice = now + Self.noticeInterval
             for peer in others { engine.send(.clustersDeleted([end]), to: peer) }
         }
-        return following.isEmpty && others.isEmpty && !engine.isLogUnread(before: end.index, of: server)
+        return following.isEmpty && others.isEmpty
     }
 
     /// Records that `peer` has confirmed the deletion of `cluster`, so that the leader stops waiting for that node.
