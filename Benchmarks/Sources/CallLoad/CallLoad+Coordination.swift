@@ -60,6 +60,7 @@ extension CallLoad {
                 group.addTask {
                     try await locks.withLock("held-\(number)") { _ in
                         hold.yield()
+                        // Hold the lock until the group is cancelled.
                         try await Task.sleep(for: .seconds(3_600))
                     }
                 }
