@@ -2,6 +2,7 @@
 
 import os
 import resource
+import sys
 import time
 from collections.abc import Callable
 from dataclasses import dataclass, field
@@ -43,6 +44,7 @@ class Meter:
             time.sleep(0.1)
             if self.cpu_seconds() - before < 0.02:
                 return
+        print("warning: the programs did not become idle, so the next cost includes background work", file=sys.stderr)
 
     def measure(
         self, name: str, action: Callable[[int], object], *, times: int = 1, is_linear: bool = False,
